@@ -2,7 +2,9 @@
 """Artemis's JMS client over Core, and ActiveMQ Classic's over OpenWire."""
 
 import itertools
+import time
 from contextlib import suppress
+from threading import Timer
 from typing import Any
 
 from jpype import JException, JObject, JString
@@ -142,10 +144,18 @@ class Core(Client):
 
     def receive(self) -> list[Answer]:
         answers: list[Answer] = []
-        # The limit ends a delivery that repeats for ever.
-        while len(answers) < 100 and (message := self.next_message()) is not None:
-            answers.append(describe(WORDS, message))
-            self.held.append(message)
+        # Core's `receiveNoWait` waits for the broker's answer without a limit, and Artemis has left one unanswered.
+        began, watchdog = time.monotonic(), Timer(3 * TIMEOUT_SECONDS, self.consumer.close)
+        watchdog.start()
+        try:
+            # The limit ends a delivery that repeats for ever.
+            while len(answers) < 100 and (message := self.next_message()) is not None:
+                answers.append(describe(WORDS, message))
+                self.held.append(message)
+            if time.monotonic() - began > watchdog.interval:
+                raise TimeoutError
+        finally:
+            watchdog.cancel()
         return answers
 
     def settle(self, how: str) -> str | None:
