@@ -18,6 +18,8 @@ pub mod ha;
 #[doc(hidden)]
 pub mod history;
 pub mod id;
+#[doc(hidden)]
+pub mod java_number;
 pub mod json;
 pub mod management;
 #[doc(hidden)]

@@ -13,6 +13,7 @@
 use super::expression::{Arithmetic, Comparison, Expression, Literal};
 use super::steps::Steps;
 use super::{Fields, Value};
+use crate::java_number::java_number;
 use std::borrow::Cow;
 use std::cell::Cell;
 use std::cmp::Ordering;
@@ -383,27 +384,8 @@ fn join<'e>(text: Cow<'e, str>, right: &Operand<'_>) -> Operand<'e> {
         Operand::Text(right) => joined.write_str(right),
         Operand::Boolean(value) => write!(joined, "{value}"),
         Operand::Integer(value) => write!(joined, "{value}"),
-        Operand::Float(value) => write_float(&mut joined, *value),
+        Operand::Float(value) => joined.write_str(&java_number(*value)),
     };
     written.expect("writing to a String cannot fail");
     Operand::Text(Cow::Owned(joined))
-}
-
-/// Java's form: at least one decimal, and scientific outside 10⁻³ … 10⁷.
-fn write_float(out: &mut String, value: f64) -> std::fmt::Result {
-    if value.is_nan() {
-        out.write_str("NaN")
-    } else if value.is_infinite() {
-        out.write_str(if value > 0.0 { "Infinity" } else { "-Infinity" })
-    } else if value == 0.0 || (1e-3..1e7).contains(&value.abs()) {
-        write!(out, "{value:?}")
-    } else {
-        let scientific = format!("{value:E}");
-        match scientific.split_once('E') {
-            Some((mantissa, exponent)) if !mantissa.contains('.') => {
-                write!(out, "{mantissa}.0E{exponent}")
-            }
-            _ => out.write_str(&scientific),
-        }
-    }
 }

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Encodes a delivery as a MESSAGE frame. The opposite direction is in `convert`.
 
-use std::fmt;
-
 use bytes::BytesMut;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::event::Delivery;
+use hind_model::java_number::java_number;
 use hind_model::message::properties::{
     CONTENT_TYPE, GROUP_ID, INGRESS_TIMESTAMP, NATIVE_MESSAGE_ID, PREFIX, ROUTING_TYPE,
     VALIDATED_USER,
@@ -117,8 +116,8 @@ fn other_headers(
     }
     let mut foreign = |name: &str, value: Value<'_>| match value {
         Value::Null => writer.foreign(name, ""),
-        Value::Float(number) if number.is_finite() => writer.foreign(name, &java_number(number)),
-        Value::Double(number) if number.is_finite() => writer.foreign(name, &java_number(number)),
+        Value::Float(number) => writer.foreign(name, &java_number(number)),
+        Value::Double(number) => writer.foreign(name, &java_number(number)),
         value => writer.foreign(name, &value.to_text()),
     };
     if others.len() < OTHERS_KEPT {
@@ -138,19 +137,6 @@ fn other_headers(
         writer.number("content-length", content.body.len());
     }
     writer.finish();
-}
-
-/// A finite number as Java prints it: always with a decimal point, and with an exponent outside of 0.001 to 10^7.
-fn java_number<T: Copy + Into<f64> + fmt::Display + fmt::UpperExp>(number: T) -> String {
-    let size = number.into().abs();
-    let mut text = match size == 0.0 || (1e-3..1e7).contains(&size) {
-        true => number.to_string(),
-        false => format!("{number:E}"),
-    };
-    if !text.contains('.') {
-        text.insert_str(text.find('E').unwrap_or(text.len()), ".0");
-    }
-    text
 }
 
 /// Starts a frame with the subscription and the ids for acknowledging [1.2 §MESSAGE].
@@ -285,16 +271,4 @@ fn is_reserved(name: &str) -> bool {
             | "receipt-id"
             | "transaction"
     )
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn floating_point_numbers_are_printed_as_in_java() {
-        let texts = [2.0, -0.0, 2.5, 0.001, 1e7, 1.25e-4].map(java_number::<f64>);
-        assert_eq!(texts, ["2.0", "-0.0", "2.5", "0.001", "1.0E7", "1.25E-4"]);
-        assert_eq!(java_number(0.1_f32), "0.1");
-    }
 }
