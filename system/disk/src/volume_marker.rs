@@ -129,14 +129,19 @@ impl VolumeMarker {
         }
         if !self.path.exists() {
             self.warn_if_replacing();
-            let _ = self
-                .new_id()
-                .and_then(|id| fs::write(&self.path, format!("{TEXT}{id}\n")));
+            let _ = self.write();
         }
         self.state = match self.path.exists() {
             true => State::Seen,
             false => State::Unused,
         };
+    }
+
+    /// Records the id at once. If the volume went away before [`Self::recognise`] had read it, its return would not be noticed.
+    fn write(&self) -> io::Result<()> {
+        let id = self.new_id()?;
+        fs::write(&self.path, format!("{TEXT}{id}\n"))?;
+        self.history.iter().try_for_each(|it| it.set_current(&id))
     }
 
     /// A directory that has had a marker may be an empty mount point now.
