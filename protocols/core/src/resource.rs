@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use hind_model::address::name::split_fqqn;
 use hind_model::address::queue_options::QueueOptionsOverrides;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::command::{self, Command, ResourceCommand};
@@ -110,7 +111,9 @@ impl Session {
     pub(crate) fn query_address(&mut self, query: &BindingQuery, cx: &mut Context<'_>) {
         let name = cx.name(&query.address);
         let address = name.bare.into();
-        let expected = Expected::Address(name.prefix);
+        // The JMS client looks for an FQQN's queue under its own name, and for any other under the destination's name.
+        let is_fqqn = split_fqqn(&name.bare).1.is_some();
+        let expected = Expected::Address(name.prefix.filter(|_| !is_fqqn));
         self.resource(ResourceCommand::QueryAddress { address }, expected, cx);
     }
 

@@ -106,4 +106,7 @@ FAULTS = [
             {"do": "close", "id": "c1"}) for by in ("core", "openwire", "amqp", "stomp")),
     fault("a new filter is reported", [QUEUE, WATCH], manage("broker", "updateQueue", {"name": MAIN, "filter-string": "colour = 'red'"}),
           {"do": "reload", "put": QUEUE | {"filter-string": "colour = 'blue'"}}),
+    fault("a Core consumer finds the queue of an FQQN with a prefix", [QUEUE, setting({"auto-create-queues": False})],
+          subscribe("core", name=f"any/{MAIN}::{MAIN}")),
+    fault("the smallest double is a STOMP header", [QUEUE], send("core", {"id": "m1", "properties": {"double": "5e-324"}}), subscribe("stomp")),
 ]
