@@ -35,7 +35,7 @@ def loses_nothing(it: Mismatch) -> bool:
 
 def address(it: Mismatch) -> str:
     """The address that the step's client names."""
-    return str(it.client.get("name", "").rpartition("/")[2].partition("::")[0])
+    return str(it.client.get("name", "").partition("?")[0].rpartition("/")[2].partition("::")[0])
 
 
 def named_queue(it: Mismatch) -> str:

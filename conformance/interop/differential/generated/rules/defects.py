@@ -91,7 +91,7 @@ RULES = [
     Rule("prefix without auto-creation", "A Core client finds an existing queue by a name with a", "result",
          lambda it: opens(it, "core") and prefix_type(it) and it.has("auto-create-queues", False) and refused(it) == (True, False)
          and it.before(f"queue|{address(it)}|address") != ABSENT, ends=True),
-    Rule("page size of a wider match", "`management-browse-page-size` also applies if a", "holds|*",
+    Rule("page size of a wider match", "`management-browse-page-size` also applies if a", "holds|*, read|*|listMessages*",
          lambda it: it.has("management-browse-page-size", 2) and sum(entry["do"] == "setting" for entry in it.entries) > 1
          and it.hind == it.artemis[:2]),
     Rule("credit with a prefix", "An AMQP sender gets no credit at a full address, also with", "result",

@@ -14,6 +14,7 @@ from differential.generated.rules.conditions import (
     has_ring,
     is_non_destructive,
     is_paging,
+    loses_nothing,
     named_queue,
     refused,
     values,
@@ -87,6 +88,9 @@ RULES = [
     Rule("duplicate at a forwarding address", "A duplicate id is checked only at the address", EFFECTS,
          lambda it: duplicate_ids(it) and it.has("forwarding-address") and not refused(it)[1]
          and (refused(it)[0] or added(it)[1] > added(it)[0]), ends=True),
+    Rule("divert of a deleted address", "A divert stays in effect when its address is deleted", EFFECTS,
+         lambda it: it.action == "send" and it.has("forwarding-address") and loses_nothing(it)
+         and any(step.get("operation") == "deleteAddress" and step["parameters"] == [address(it), True] for step in it.steps), ends=True),
     Rule("routing at the commit", "The sends of a transaction are routed at its commit,", "queue|*|messagesAdded",
          lambda it: it.action == "decide" and it.step["how"] == "commit"
          and (it.hind > it.artemis or it.has("operation", "destroyDivert", "createDivert") or it.has("enabled", False)), ends=True),

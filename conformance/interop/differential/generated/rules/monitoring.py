@@ -2,7 +2,7 @@
 """Known differences in the results of read-only management operations, and in notifications."""
 
 from differential.generated.mismatch import Mismatch, Rule
-from differential.generated.rules.conditions import is_paging, values
+from differential.generated.rules.conditions import is_paging, refused, values
 from differential.part import ABSENT
 
 LISTS = "read|*|listMessages*, read|*|browse/*"
@@ -100,6 +100,8 @@ RULES = [
          lambda it: not it.hind and (it.has("non-destructive", True) or it.consumer(it.subject[2:].split(".")[0]).get("by") == "mqtt")),
     Rule("duplicate id without a route", "A message that reaches no queue leaves its duplicate id", "read|*|currentDuplicateIdCacheSize",
          lambda it: it.hind > it.artemis and it.subject not in values(it, "queue", "address")[0].values(), ends=True),
+    Rule("duplicate id of a refused message", "A refused message leaves no duplicate id", "read|*|currentDuplicateIdCacheSize",
+         lambda it: it.action == "send" and refused(it) == (True, True) and it.hind < it.artemis, ends=True),
     Rule("original composite destination", "`__HDR_ORIG_DESTINATION` of a composite", "message|*__HDR_ORIG_DESTINATION",
          lambda it: it.hind.replace("queue://", "").replace("topic://", "") == it.artemis),
     Rule("FQQN of a multicast queue", "For a multicast queue, `CONSUMER_CREATED` has the address", "notification|*|_AMQ_Address",

@@ -103,6 +103,9 @@ RULES = [
     Rule("anycast subscription", "The queue of a subscription is multicast", "queue|*|routingType",
          lambda it: it.action == "subscribe" and it.has("default-queue-routing-type", "ANYCAST")
          and it.both(it.field) == ("ANYCAST", "MULTICAST"), ends=True),
+    Rule("MQTT queue on both types", "A publication creates no anycast queue on an address", "queue|*|routingType",
+         lambda it: it.action == "send" and it.by == "mqtt" and (it.artemis, it.hind) == ("ANYCAST", ABSENT) and "," in address_types(it),
+         ends=True),
     Rule("MQTT on both types", "A publication reaches the queues of both routing", "queue|*|messagesAdded",
          lambda it: it.action == "send" and it.by == "mqtt" and it.artemis == 0 and it.hind <= len(it.step["messages"])
          and ("," in it.both(f"address|{it.queue('address')}|routingTypes")[1] or it.queue("address")[-1] in "#*"
@@ -127,6 +130,9 @@ RULES = [
     Rule("prefix through a divert", "If a prefix contradicts the kind of a destination, the", "queue|*|messagesAdded",
          lambda it: opens(it, "openwire") and prefix_type(it) not in (None, asked_type(it)) and it.has("routing-type", "PASS")
          and is_forwarded_to(it) and it.queue("routingType") == asked_type(it), ends=True),
+    Rule("divert in place of an address", "An address that has a divert needs no queue", "address|*|routingTypes",
+         lambda it: it.action == "send" and it.artemis == ABSENT and it.subject == address(it) and has_only_diverts(it)
+         and it.has("auto-create-addresses", False), ends=True),
     Rule("divert in place of a queue", "An address that has a divert needs no queue", "result",
          lambda it: it.action == "send" and refused(it)[0] and has_only_diverts(it)
          and (it.has("auto-create-queues", False) or it.has("auto-create-addresses", False)), ends=True),
@@ -143,7 +149,7 @@ RULES = [
          ends=True),
     Rule("name of a composite destination", "A composite destination of OpenWire creates no queue", f"{BINDINGS}, told|BINDING_ADDED|*",
          lambda it: opens(it, "openwire") and "," in it.subject and it.hind == ABSENT),
-    Rule("AMQP FQQN without auto-creation", "An AMQP subscriber of a missing FQQN is refused unless", "result",
-         lambda it: it.action == "subscribe" and it.by == "amqp" and named_queue(it) and it.has("auto-create-queues", False)
+    Rule("FQQN without auto-creation", "An AMQP or OpenWire subscriber of a missing FQQN is refused unless", "result",
+         lambda it: it.action == "subscribe" and opens(it, "amqp", "openwire") and named_queue(it) and it.has("auto-create-queues", False)
          and it.before(f"queue|{named_queue(it)}|address") == ABSENT and refused(it) == (False, True), ends=True),
 ]
