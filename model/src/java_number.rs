@@ -41,10 +41,10 @@ mod tests {
             "NaN",
             "-Infinity",
         ] {
-            assert_eq!(java_number(text.parse::<f64>().unwrap()), text);
+            assert_eq!(java_number(text.parse::<f64>().expect("a number")), text);
         }
         for text in ["0.1", "1.4E-45", "2.8E-45"] {
-            assert_eq!(java_number(text.parse::<f32>().unwrap()), text);
+            assert_eq!(java_number(text.parse::<f32>().expect("a number")), text);
         }
     }
 }
