@@ -112,7 +112,7 @@ impl Session {
         let name = cx.name(&query.address);
         let address = name.bare.into();
         // The JMS client looks for an FQQN's queue under its own name, and for any other under the destination's name.
-        let is_fqqn = split_fqqn(&name.bare).1.is_some();
+        let is_fqqn = split_fqqn(name.bare).1.is_some();
         let expected = Expected::Address(name.prefix.filter(|_| !is_fqqn));
         self.resource(ResourceCommand::QueryAddress { address }, expected, cx);
     }
