@@ -255,7 +255,8 @@ impl Applied<'_> {
     }
 }
 
-/// Whether a site that has lost data has [provided](Applied::provide_queues) the queue for the events that had waited for that site.
+/// Whether this site is behind, and the queue looks as [`Applied::provide_queues`] creates it. No record marks such a queue, so a
+/// client's queue without a user, a filter and options counts too.
 fn lacks_definition(store: &Store, queue: &Queue, event: &MirrorEvent<'_>) -> bool {
     let record = queue.record();
     store.peer_site(event.via).is_some_and(PeerSite::is_behind)
