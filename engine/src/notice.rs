@@ -70,6 +70,12 @@ pub enum Notice {
         /// The reason.
         why: String,
     },
+    /// A merge has ended, but the kept publications wait for a further broker of the set.
+    #[doc(hidden)]
+    KeptPublicationsWait {
+        /// Their number.
+        messages: u64,
+    },
     /// The publications that are kept while the pair may be split have reached their limit.
     #[doc(hidden)]
     KeptPublicationsFull {

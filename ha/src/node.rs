@@ -234,6 +234,8 @@ impl Node {
             }
             self.finish(now, effects);
         }
+        // After the requests, because `forgetAbsentBrokers` lowers the number.
+        self.store_set_size(now, effects);
         self.collect_answers();
         self.advance_links(now, effects);
         self.checkpoint_if_due(now.monotonic, effects);

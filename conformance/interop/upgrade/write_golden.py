@@ -432,6 +432,21 @@ def write_pair(program: Path, folder: Path, level: int) -> None:
         writer.save(folder / "pair.json", node_id=node_id)
 
 
+def write_set(program: Path, folder: Path) -> None:
+    """The killed primary of a set of three, whose spare has replaced its replica."""
+    first, second = free_offset(), free_offset()
+    with Instance(program, first, "primary", second) as primary, Instance(program, second, "backup", first) as backup:
+        spare = Instance(program, free_offset(), "backup", first)
+        spare.ready = "Waiting as a spare"
+        with spare:
+            backup.kill9()
+            spare.wait_for(IN_SYNC, 0)
+            primary.wait_for("rises to format level 6", 0)
+            Writer(primary).stomp.put("set", "synced")
+            primary.kill9()
+            primary.save(folder / "set")
+
+
 def cluster_state(node: Instance, member: Instance) -> None:
     """Remote bindings, a group, deletions of retained messages, a connector and a bridge."""
     with Stomp(node.port()) as here, Stomp(member.port()) as there:
@@ -788,6 +803,8 @@ def main() -> None:
         added = {"owners": lambda: write_owners(options.hind, folder), "counts": lambda: write_counts(options.hind, folder),
                  "stand-in": lambda: write_stand_in(options.hind, folder), "site-main": lambda: write_sites(options.hind, folder)}
         writers, names = writers | added, list(added)
+    if options.level == 6:
+        writers, names = writers | {"set": lambda: write_set(options.hind, folder)}, ["set"]
     if not set(options.only or []) <= set(writers):
         parser.error(f"--only takes some of: {' '.join(writers)}")
     missing = [writers[name] for name in options.only or names if not (folder / name).exists()]

@@ -70,7 +70,8 @@ ADDED = {"explainClient",
          "deleteMqttSession", "browseMessage", "browseMessageBody", "browseMessages", "countMessagesByOrigin", "listClusterNodes", "forgetNode",
          "listBrokerConnectionLinks", "startReplay", "listReplays", "cancelReplay", "listHistories", "getHistoryInfo", "browseHistory",
          "purgeHistory", "removeStoredOffset", "setStoredOffset", "compareMirror", "takeOverMirrors", "standByForMirrors",
-         "setMqttSessionOwner", "getSiteStatus", "switchSite", "explainConfiguration", "removeSavedChange"}
+         "setMqttSessionOwner", "getSiteStatus", "switchSite", "explainConfiguration", "removeSavedChange",
+         "forgetAbsentBrokers"}
 
 
 @pytest.fixture(scope="module")

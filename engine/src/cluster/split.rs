@@ -121,6 +121,15 @@ impl Split {
         true
     }
 
+    /// Logs that the copies, if there are any, wait for an absent broker.
+    pub fn report_wait(&self, turn: &mut Turn<'_>) {
+        if self.messages > 0 {
+            turn.notices.push(Notice::KeptPublicationsWait {
+                messages: self.messages,
+            });
+        }
+    }
+
     /// No copy is left.
     pub fn clear(&mut self) {
         (self.messages, self.bytes, self.due) = (0, 0, None);

@@ -15,7 +15,7 @@ use crate::address::divert::Diverts;
 use crate::journal::Level;
 use crate::journal::file::File;
 use crate::journal::record::merged::Progress;
-use crate::journal::record::{Heuristic, Record};
+use crate::journal::record::{Heuristic, Record, Row, RowKey};
 use crate::management::client_events::ClientEvent;
 use crate::management::connection_router::RouterReport;
 use crate::management::facts::{Backup, LockState, NodeRequest};
@@ -225,6 +225,26 @@ impl Engine {
         self.cluster.split.set_possible(may_be_split);
     }
 
+    /// The stored number of brokers in a set with spares; 0 if none is stored.
+    #[doc(hidden)]
+    pub fn set_size(&self) -> u8 {
+        match self.store.cluster_entries().row(RowKey::SetSize) {
+            Some(Row::SetSize(brokers)) => *brokers,
+            _ => 0,
+        }
+    }
+
+    /// Stores the number of brokers in the set, unless the replica may lack format level 6. Returns whether it did.
+    #[doc(hidden)]
+    pub fn store_set_size(&mut self, brokers: u8, turn: &mut Turn<'_>) -> bool {
+        let is_allowed = turn.storage.allows(Level::SIXTH);
+        if is_allowed {
+            let record = self.store.row_record(Row::SetSize(brokers), 0, turn);
+            self.store.write(None, &[record], true, turn);
+        }
+        is_allowed
+    }
+
     /// Takes the pending requests that the node or the host must carry out.
     pub fn take_node_requests(&mut self) -> Vec<NodeRequest> {
         let mut requests = self.management.take_node_requests();
@@ -259,6 +279,12 @@ impl Engine {
     #[doc(hidden)]
     pub fn end_split(&mut self) {
         self.cluster.split.end_merge();
+    }
+
+    /// Logs that the kept publications, if there are any, wait for an absent broker.
+    #[doc(hidden)]
+    pub fn report_kept_publications(&self, turn: &mut Turn<'_>) {
+        self.cluster.split.report_wait(turn);
     }
 
     /// Allocates an id for the body of a large message that is being merged.

@@ -24,7 +24,8 @@ impl Level {
     /// Adds the owners of MQTT sessions and XA branches, the setting that preserves delivery counts, and stand-ins.
     #[doc(hidden)]
     pub const FIFTH: Self = Self(5);
-    /// Adds the report of a stalled disk, and frames in parts, between the brokers of a pair; and the mark of a trial restore.
+    /// Adds the report of a stalled disk, and frames in parts, between the brokers of a pair; the size of a set; and the mark of a
+    /// trial restore.
     #[doc(hidden)]
     pub const SIXTH: Self = Self(6);
     /// The highest level that this build reads and writes.

@@ -111,4 +111,7 @@ pub enum NodeRequest {
     /// Begin or continue the archive of `hind backup`.
     #[doc(hidden)]
     Archive(super::archive::ArchiveRequest),
+    /// Count only the linked brokers as those of the set.
+    #[doc(hidden)]
+    ForgetAbsentBrokers,
 }

@@ -37,6 +37,7 @@ impl Node {
         pair.know_peer_synced(self.storage.peer_synced());
         pair.know_store_level(self.storage.level());
         pair.know_oldest(self.storage.oldest());
+        pair.know_set_size(self.engine.set_size());
         let mut orders = Vec::new();
         let mut view = View {
             now: now.monotonic,
@@ -139,6 +140,18 @@ impl Node {
         if self.activation.serves() {
             let replication = self.replication.as_mut().expect(PAIRED);
             replication.apply_merge_items(now, &mut self.storage, &mut self.engine, effects);
+        }
+    }
+
+    /// M12: writes the number of brokers to the journal, if the set has grown.
+    pub(super) fn store_set_size(&mut self, now: Now, effects: &mut Effects) {
+        let brokers = (self.replication.as_ref()).and_then(|it| it.pair().unstored_set_size());
+        if let Some(brokers) = brokers
+            && self.is_running_jobs()
+            && (self.engine).store_set_size(brokers, &mut effects.turn(now, &mut self.storage))
+        {
+            self.paired().pair_mut().know_set_size(brokers);
+            self.finish(now, effects);
         }
     }
 

@@ -12,6 +12,7 @@ use crate::archive::Serving;
 use crate::effect::{Effects, HostCommand};
 use crate::identity::IDENTIFIED;
 use crate::members::Own;
+use crate::pair::Pair;
 
 impl Node {
     /// Continues `hind backup`. It follows [`Node::finish`], when the journal and the state name the same files.
@@ -81,6 +82,9 @@ impl Node {
                     });
             }
             NodeRequest::Forget(node) => self.membership.forget(own, &node, effects),
+            NodeRequest::ForgetAbsentBrokers => {
+                self.decide(now, effects, Pair::forget_absent_brokers)
+            }
             NodeRequest::Meet(member) => {
                 self.membership
                     .on_announcement(own, member, now.monotonic, effects)

@@ -11,7 +11,6 @@ use hind_model::ordered::OrderedMap;
 
 use super::order::View;
 use super::{Peer, send};
-use crate::identity::HistoryEntry;
 use crate::peer::{LinkId, Message};
 
 /// The most addresses that are remembered, and the most that are sent.
@@ -88,23 +87,16 @@ impl KnownBrokers {
         self.sent.0.len() > 2
     }
 
-    /// On the active broker of a set with spares: whether a broker is absent, or has an epoch that is not merged.
-    pub fn has_unaccounted(
-        &self,
-        links: &OrderedMap<LinkId, Peer>,
-        history: &[HistoryEntry],
-    ) -> bool {
-        let is_ours =
-            |theirs: &HistoryEntry| history.iter().rev().any(|it| it.branch == theirs.branch);
-        // The replica's `Hello` is from before it joined.
-        let in_sync = history.last().map_or(&[][..], |it| &it.in_sync);
-        let is_accounted = |address: &Arc<str>| {
-            links.values().filter_map(|it| it.hello.as_ref()).any(|it| {
-                // A history still names the epochs that a merge has cut off.
-                let last = it.history.iter().rfind(|entry| entry.first <= it.end);
-                it.address == *address && (in_sync.contains(&it.broker) || last.is_none_or(is_ours))
-            })
-        };
-        self.has_spares() && !self.sent.0[1..].iter().all(is_accounted)
+    /// On the active broker: the addresses of the other brokers in a set with spares.
+    pub fn others(&self) -> &[Arc<str>] {
+        match self.has_spares() {
+            true => &self.sent.0[1..],
+            false => &[],
+        }
+    }
+
+    /// Forgets the brokers that have no link.
+    pub fn forget(&mut self) {
+        self.remembered.clear();
     }
 }

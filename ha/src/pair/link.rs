@@ -45,6 +45,8 @@ pub(super) struct Peer {
     pub has_tail: bool,
     /// It has become this broker's replica.
     pub has_joined: bool,
+    /// The size that the set would have had with it, while it had no node id.
+    pub set_size: u8,
     /// The last `Files` that it has sent, and the last that it was sent.
     pub files: Option<Arc<SharedFiles>>,
     pub sent_files: Option<Arc<SharedFiles>>,
@@ -73,6 +75,7 @@ impl Peer {
             admission: Admission::Open,
             has_tail: false,
             has_joined: false,
+            set_size: 0,
             files: None,
             sent_files: None,
             sent_members: Arc::default(),

@@ -47,6 +47,7 @@ mod port;
 mod probe;
 mod refusal_log;
 mod role;
+mod set_size;
 mod spares;
 mod stall;
 mod status;
@@ -83,6 +84,7 @@ use port::Port;
 use probe::Probe;
 use refusal_log::RefusalLog;
 pub use role::{AfterHandOver, Role};
+use set_size::SetSize;
 use spares::{Admission, Reservation};
 use topology::ClientTopology;
 
@@ -122,6 +124,7 @@ pub struct Pair {
     was_spare: bool,
     port: Port,
     known: KnownBrokers,
+    size: SetSize,
     writing: Option<AfterWrite>,
     /// Messages that arrived during a write of `node.state`.
     held: VecDeque<(LinkId, Message)>,
@@ -194,6 +197,7 @@ impl Pair {
             torn_tail: None,
             port: Port::default(),
             known: KnownBrokers::default(),
+            size: SetSize::default(),
             writing: None,
             held: VecDeque::new(),
             granted_until: Instant::default(),
@@ -325,6 +329,7 @@ impl Pair {
         if self.serves() {
             self.known
                 .announce(&self.settings.address, &self.links, view);
+            self.review_set_size();
         }
         self.review_return(view.state);
         self.update_port(view);

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The state machine's part of a [`PairStatus`].
 
+use std::sync::Arc;
+
 use hind_engine::journal::Level;
 use hind_engine::management::facts::Backup;
 
 use super::{Pair, Role};
-use crate::identity::NodeState;
+use crate::identity::{HistoryEntry, NodeState};
+use crate::peer::Hello;
 use crate::policy::IsolationPolicy;
 use crate::status::PairStatus;
 
@@ -45,16 +48,42 @@ impl Pair {
 
     /// On an active broker with a partner: whether the set has a further broker.
     pub(crate) fn has_spares(&self) -> bool {
-        self.misses_primary() || self.known.has_spares()
+        self.misses_primary() || self.known.has_spares() || self.size.brokers() > 2
+    }
+
+    /// On an active broker with a partner: whether a further broker of the set has no link.
+    pub(crate) fn lacks_link(&self) -> bool {
+        self.misses(|_| true)
     }
 
     /// Whether a broker of the set is absent or not merged.
     fn misses_broker(&self, state: &NodeState) -> bool {
-        self.misses_primary() || self.known.has_unaccounted(&self.links, &state.history)
+        let history = &state.history;
+        let is_ours =
+            |theirs: &HistoryEntry| history.iter().rev().any(|it| it.branch == theirs.branch);
+        // The replica's `Hello` is from before it joined.
+        let in_sync = history.last().map_or(&[][..], |it| &it.in_sync);
+        self.misses(|hello| {
+            // A history still names the epochs that a merge has cut off.
+            let last = hello.history.iter().rfind(|it| it.first <= hello.end);
+            in_sync.contains(&hello.broker) || last.is_none_or(is_ours)
+        })
     }
 
-    /// A restart forgets the addresses of absent brokers, but each set has a primary.
-    fn misses_primary(&self) -> bool {
+    /// Whether a broker of the set has no link that passes a test.
+    fn misses(&self, passes: impl Fn(&Hello) -> bool) -> bool {
+        let is_present = |address: &Arc<str>| {
+            let mut hellos = self.links.values().filter_map(|it| it.hello.as_ref());
+            hellos.any(|it| it.address == *address && passes(it))
+        };
+        let size = self.size.brokers();
+        self.misses_primary()
+            || !self.known.others().iter().all(is_present)
+            || size > 2 && self.count_brokers(|it| it.hello.as_ref().is_some_and(&passes)) < size
+    }
+
+    /// Each set has a primary, also if its size is not stored.
+    pub(super) fn misses_primary(&self) -> bool {
         let mut hellos = self.links.values().filter_map(|it| it.hello.as_ref());
         !self.settings.primary && !hellos.any(|it| it.primary)
     }

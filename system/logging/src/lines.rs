@@ -176,7 +176,12 @@ impl Announcer {
             )),
             Notice::KeptPublicationsFull { messages: count } => peers::KEPT_PUBLICATIONS_FULL.line(format!(
                 "This broker has kept {count} publications for subscriptions that it may not know, and keeps no more. A subscription \
-                 that only its peer or an absent cluster node has will miss further messages; start that broker, or replace it"
+                 that only its peer or an absent cluster node has will miss further messages; start that broker, or replace it. \
+                 If a spare is gone for good, run `hind manage broker forgetAbsentBrokers`"
+            )),
+            Notice::KeptPublicationsWait { messages: count } => peers::KEPT_PUBLICATIONS_WAIT.line(format!(
+                "A broker of this set is absent or not merged, so {count} publications from the split brain stay kept. Subscriptions that \
+                 missed them get them when that broker is back. If it is gone for good, run `hind manage broker forgetAbsentBrokers`"
             )),
             Notice::UnreadableSkipped { queue, count } => messages::UNREADABLE_SKIPPED.line(format!(
                 "A browser or management operation skipped {count} messages of queue {queue}, because their page file is damaged \

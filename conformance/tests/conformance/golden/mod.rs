@@ -5,12 +5,15 @@ mod peer_stream;
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use hind_engine::journal::Level;
 
 /// The highest record kind of each level, from level 1 on.
-const LAST_KINDS: [u8; 6] = [36, 36, 45, 49, 57, 57];
+const LAST_KINDS: [u8; 6] = [36, 36, 45, 49, 57, 63];
+/// Level 5 also has these kinds. Their golden bytes are in the unit tests of `engine/src/journal/record`.
+const UNRECORDED_KINDS: RangeInclusive<u8> = 58..=62;
 
 /// The brokers whose stores have a level. From level 4 on, they have only what the level adds.
 fn brokers(level: usize) -> &'static [&'static str] {
@@ -18,8 +21,7 @@ fn brokers(level: usize) -> &'static [&'static str] {
         ..=3 => &["single", "primary", "backup"],
         4 => &["quiet", "source", "standby", "owner", "drained"],
         5 => &["owners", "counts", "stand-in", "site-main", "site-spare"],
-        // Level 6 adds nothing on disk.
-        _ => &[],
+        _ => &["set"],
     }
 }
 
@@ -86,6 +88,8 @@ fn the_journals_of_every_level_hold_every_record_kind_of_that_level() {
                 }
             }
         }
-        assert_eq!(kinds, (1..=last).collect(), "level {number}");
+        kinds.retain(|it| !UNRECORDED_KINDS.contains(it));
+        let expected = (1..=last).filter(|it| !UNRECORDED_KINDS.contains(it));
+        assert_eq!(kinds, expected.collect(), "level {number}");
     }
 }

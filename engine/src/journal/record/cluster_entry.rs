@@ -25,7 +25,7 @@ pub enum Table {
     MirrorSpans = 8,
     RouterTargets = 9,
     Stamps = 10,
-    /// This table and the later ones have record kinds of their own, because they need level 5.
+    /// This table and the later ones have record kinds of their own, because they need level 5 or above.
     PreservedCounts = 11,
     StandIns = 12,
     PeerSites = 13,
@@ -43,11 +43,12 @@ pub enum Table {
     Incarnations = 24,
     LinkedQueues = 25,
     SubscriptionMarks = 26,
+    SetSize = 27,
 }
 
 impl Table {
     /// Every table, by number.
-    pub(crate) const ALL: [Self; 27] = [
+    pub(crate) const ALL: [Self; 28] = [
         Self::Groups,
         Self::Deletions,
         Self::ScaleDowns,
@@ -75,6 +76,7 @@ impl Table {
         Self::Incarnations,
         Self::LinkedQueues,
         Self::SubscriptionMarks,
+        Self::SetSize,
     ];
     /// The tables that format level 2 can store.
     pub(crate) const OF_LEVEL_2: [Self; 5] = *Self::ALL.first_chunk().expect("the first five");
@@ -125,6 +127,7 @@ impl ClusterEntry {
             Table::ReceivedSends => kind::RECEIVED_SEND,
             Table::Incarnations => kind::INCARNATION,
             Table::LinkedQueues => kind::LINKED_QUEUE,
+            Table::SetSize => kind::SET_SIZE,
             _ => kind::CLUSTER_ENTRY,
         }
     }
@@ -141,7 +144,7 @@ impl ClusterEntry {
             Row::ReplacedValue(queue, message) => out.u64s([queue.0, message.0]),
             Row::Subscription(mark) => mark.encode(out),
             Row::ReceivedSend(row) => row.encode(out),
-
+            Row::SetSize(brokers) => out.u8(*brokers),
             Row::Incarnation { first, random } => out.u64s([*first, *random]),
             Row::LinkedQueue(queue) | Row::StandIn(queue) | Row::MirrorTransaction(queue) => {
                 out.u64(queue.0)
@@ -213,6 +216,12 @@ impl ClusterEntry {
         let (id, millis, lead) = (SettingId(from.u64()?), from.u64()?, from.u64()?);
         from.end()?;
         Some(Self::new(id, 0, Row::RankClock { millis, lead }))
+    }
+
+    pub(super) fn decode_set_size(mut from: Reader<'_>) -> Option<Self> {
+        let (id, brokers) = (SettingId(from.u64()?), from.u8()?);
+        from.end()?;
+        Some(Self::new(id, 0, Row::SetSize(brokers)))
     }
 
     pub(super) fn decode_replaced_value(mut from: Reader<'_>) -> Option<Self> {

@@ -66,8 +66,9 @@ pub const RECEIVED_SEND: u8 = 59;
 pub const INCARNATION: u8 = 60;
 pub const LINKED_QUEUE: u8 = 61;
 pub const SUBSCRIPTION_MARK: u8 = 62;
+pub const SET_SIZE: u8 = 63;
 /// The highest kind of this build.
-pub const LAST: u8 = SUBSCRIPTION_MARK;
+pub const LAST: u8 = SET_SIZE;
 
 /// The lowest level that reads a kind. Kinds are numbered in the order in which they were added.
 pub fn level(kind: u8) -> Level {
@@ -75,7 +76,8 @@ pub fn level(kind: u8) -> Level {
         ..=MERGED => Level::FIRST,
         CLUSTER_ENTRY..=HISTORY_REMOVED => Level::THIRD,
         HISTORY_REWRITTEN..=DRAINED => Level::FOURTH,
-        _ => Level::FIFTH,
+        OWNER..=SUBSCRIPTION_MARK => Level::FIFTH,
+        _ => Level::SIXTH,
     }
 }
 

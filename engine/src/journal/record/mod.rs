@@ -408,6 +408,7 @@ impl Record {
                 Self::ClusterEntry(ClusterEntry::decode_queue(from, Row::LinkedQueue)?)
             }
             kind::RANK_CLOCK => Self::ClusterEntry(ClusterEntry::decode_rank_clock(from)?),
+            kind::SET_SIZE => Self::ClusterEntry(ClusterEntry::decode_set_size(from)?),
             kind::REPLACED_VALUE => Self::ClusterEntry(ClusterEntry::decode_replaced_value(from)?),
             kind::RECEIVED_SEND => {
                 Self::ClusterEntry(received_send::ReceivedSend::decode_entry(from)?)

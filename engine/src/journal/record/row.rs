@@ -104,6 +104,8 @@ pub(crate) enum Row {
     Tombstone(Tombstone),
     /// A long transaction is open on this queue of a mirror. The entry's id is its number.
     MirrorTransaction(QueueId),
+    /// How many brokers replicate this journal in turn, if they are more than two.
+    SetSize(u8),
 }
 
 /// What tells a [`Row`] from all others.
@@ -134,6 +136,7 @@ pub(crate) enum RowKey<'a> {
     PeerSite(&'a str),
     Tombstone(Deleted, &'a str),
     MirrorTransaction(QueueId),
+    SetSize,
 }
 
 /// The target that takes the messages of a node.
@@ -278,6 +281,7 @@ impl<'a> RowKey<'a> {
             Self::PeerSite(_) => Table::PeerSites,
             Self::Tombstone(..) => Table::Tombstones,
             Self::MirrorTransaction(_) => Table::MirrorTransactions,
+            Self::SetSize => Table::SetSize,
         }
     }
 
@@ -292,7 +296,7 @@ impl<'a> RowKey<'a> {
             | Self::Stamps(text)
             | Self::PeerSite(text)
             | Self::PreservedCount(text) => text.into(),
-            Self::RankClock => "".into(),
+            Self::RankClock | Self::SetSize => "".into(),
             Self::ReplacedValue(queue, message) => format!("{queue} {}", message.0).into(),
             Self::ReceivedSend(digest) => format!("{digest:x}").into(),
 
@@ -356,6 +360,7 @@ impl Row {
             Self::PeerSite(it) => RowKey::PeerSite(&it.node),
             Self::Tombstone(it) => RowKey::Tombstone(it.of, &it.name),
             Self::MirrorTransaction(queue) => RowKey::MirrorTransaction(*queue),
+            Self::SetSize(_) => RowKey::SetSize,
         }
     }
 
@@ -404,6 +409,7 @@ impl Row {
             | Self::MirrorTransaction(_) => "".into(),
             Self::PeerSite(it) => format!("{} {}", it.checkpoint, it.their_checkpoint).into(),
             Self::RankClock { millis, lead } => format!("{millis} {lead}").into(),
+            Self::SetSize(brokers) => brokers.to_string().into(),
         }
     }
 
@@ -471,6 +477,7 @@ impl Row {
             | Table::ReceivedSends
             | Table::Incarnations
             | Table::LinkedQueues
+            | Table::SetSize
             | Table::RankClock => return None,
         })
     }

@@ -411,7 +411,7 @@ fn all() -> Vec<Record> {
     records
 }
 
-fn of_sites() -> [Record; 10] {
+fn of_sites() -> [Record; 11] {
     let former = |node: &str, is_complete| {
         vec![sites::FormerNode {
             node: node.into(),
@@ -467,6 +467,7 @@ fn of_sites() -> [Record; 10] {
         (0, Row::PeerSite(peer.into())),
         (82, Row::Tombstone(tombstone)),
         (0, Row::MirrorTransaction(QueueId(84))),
+        (0, Row::SetSize(3)),
         (0, Row::MirrorCopy(CopyRow::Claim(89, 90, claim))),
         (
             0,

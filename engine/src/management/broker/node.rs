@@ -6,6 +6,7 @@ use std::sync::Arc;
 use hind_model::json::Json;
 
 use crate::failure::Failure;
+use crate::journal::record::RowKey;
 use crate::management::Management;
 use crate::management::facts::{Backup, NodeRequest};
 use crate::management::handler::{Handler, operation};
@@ -22,6 +23,14 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
             ));
         }
         management.node_requests.push(NodeRequest::FailOver);
+        Ok(Json::Null)
+    }),
+    operation("forgetAbsentBrokers", |call, (), _| {
+        let store = &mut call.router.store;
+        let removal = store.cluster_entries().removal(RowKey::SetSize);
+        store.write(Some(call.from), removal.as_slice(), true, call.turn);
+        call.management
+            .request_of_node(NodeRequest::ForgetAbsentBrokers);
         Ok(Json::Null)
     }),
     // As in Artemis, it has no effect without a shared store.

@@ -203,3 +203,13 @@ fn a_stand_in_names_its_queue() {
         assert_eq!(Vec::from_iter(marked), [queue.expect("the queue")]);
     }
 }
+
+#[test]
+fn the_journal_of_a_set_has_its_size() {
+    let records = records("level-6", "set");
+    let sizes = records.iter().filter_map(|it| match it {
+        Record::ClusterEntry(it) if it.table() == Table::SetSize => Some(it.texts().1),
+        _ => None,
+    });
+    assert_eq!(Vec::from_iter(sizes), ["3"]);
+}

@@ -107,6 +107,8 @@ impl IncomingMerge {
                     // M11: a third broker may have a tail too.
                     if !pair.has_spares() {
                         engine.end_split();
+                    } else if pair.lacks_link() {
+                        engine.report_kept_publications(turn);
                     }
                     let taken = self.taking.counts();
                     effects.turnings.push(HaEvent::TookOver(taken));

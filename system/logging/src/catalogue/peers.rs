@@ -61,7 +61,11 @@ subject! {
     KEPT_PUBLICATIONS_FULL = HIND5113, Warn, ends: Event,
         meaning: "A broker that may be in a split brain, or a cluster node that has just started, has reached the limit of the \
             publications that it keeps. A subscription that only its peer or an absent node has will miss further messages.",
-        action: "Start that broker, or replace it.";
+        action: "Start that broker, or replace it. If a spare is gone for good, [remove it](../guides/ha.md#further-backups).";
+    KEPT_PUBLICATIONS_WAIT = HIND5114, Warn, ends: Event,
+        meaning: "A merge has ended, but a further broker of the set is absent or not merged. The \
+            [kept publications](pairs.md#subscriptions-in-a-split-brain) reach their subscriptions only when that broker is back.",
+        action: "Start that broker. If it is gone for good, [remove it](../guides/ha.md#further-backups).";
     COPY_REFUSED = HIND5120, Error, ends: Silence,
         meaning: "A second broker has the node id of one that is linked to this broker and answers. This broker keeps the first and \
             refuses the second. The line repeats every 10 minutes.",
