@@ -7,6 +7,7 @@ from differential.generated.rules.conditions import (
     EFFECTS,
     added,
     address,
+    address_types,
     any_queue,
     is_forwarded_to,
     is_non_destructive,
@@ -93,7 +94,7 @@ RULES = [
          and it.before(f"queue|{address(it)}|address") != ABSENT, ends=True),
     Rule("page size of a wider match", "`management-browse-page-size` also applies if a", "holds|*, read|*|listMessages*",
          lambda it: it.has("management-browse-page-size", 2) and sum(entry["do"] == "setting" for entry in it.entries) > 1
-         and it.hind == it.artemis[:2]),
+         and (it.hind == it.artemis[:2] or (it.name == "listMessages/1" and it.hind == it.artemis[:len(it.hind)]))),
     Rule("credit with a prefix", "An AMQP sender gets no credit at a full address, also with", "result",
          lambda it: prefix_type(it) and it.both("result") == ("refused: rejected amqp:resource-limit-exceeded", "refused: no credit")),
     Rule("dead notifications", "A notification that no queue takes is not dead-lettered", "queue|*|messagesAdded",
@@ -126,4 +127,14 @@ RULES = [
          lambda it: is_non_destructive(it) and it.action == "subscribe" and misses(it)
          and all(any(message["id"] in got for answer in it.of_artemis[:it.number] for field, got in answer.items()
                      if field.startswith("got|")) for message in misses(it)), ends=True),
+    Rule("non-destructive message counts twice", "A message of a non-destructive queue counts once, and", "queue|*|messageCount",
+         lambda it: is_non_destructive(it) and it.action == "send" and it.artemis > it.hind
+         and it.hind == it.of_hind[it.number - 1].get(it.field, 0) + it.beside("messagesAdded")[0], ends=True),
+    Rule("queue that is no longer exclusive", "A queue that is no longer exclusive delivers at once", "got|*",
+         lambda it: it.action == "updateQueue" and it.step["parameters"][0].get("exclusive") is False and it.artemis == ABSENT, ends=True),
+    Rule("first of a group is large", "A large message gets the property `group-first-key` too", "* first",
+         lambda it: it.message.get("large") and it.artemis == ABSENT and it.hind == "Boolean True"),
+    Rule("anycast prefix on a topic of MQTT", "An AMQP consumer's anycast prefix adds that type", "result",
+         lambda it: it.action == "subscribe" and prefix_type(it) == "ANYCAST" and address_types(it) == "MULTICAST"
+         and it.both("result") == ("refused: detach amqp:internal-error", "ok"), ends=True),
 ]

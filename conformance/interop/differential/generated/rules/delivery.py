@@ -91,6 +91,10 @@ RULES = [
     Rule("divert of a deleted address", "A divert stays in effect when its address is deleted", EFFECTS,
          lambda it: it.action == "send" and it.has("forwarding-address") and loses_nothing(it)
          and any(step.get("operation") == "deleteAddress" and step["parameters"] == [address(it), True] for step in it.steps), ends=True),
+    Rule("reload deletes an address with a divert", "`config-delete-addresses` also deletes an address that has a divert",
+         "address|*|routingTypes",
+         lambda it: it.action == "reload" and it.step.get("remove") == it.subject and it.hind == ABSENT
+         and it.has("config-delete-addresses", "FORCE") and it.has("forwarding-address"), ends=True),
     Rule("routing at the commit", "The sends of a transaction are routed at its commit,", "queue|*|messagesAdded",
          lambda it: it.action == "decide" and it.step["how"] == "commit"
          and (it.hind > it.artemis or it.has("operation", "destroyDivert", "createDivert") or it.has("enabled", False)), ends=True),

@@ -79,6 +79,13 @@ RULES = [
          "*|header JMSXGroupID, *|header destination-type",
          lambda it: adds(it, it.message.get("group") if key(it) == "JMSXGroupID" else "CAST")),
     Rule("high priority", "A priority above 9 counts as 9", "* _HIND_AMQP_PRIORITY", lambda it: adds(it, it.message.get("priority"))),
+    Rule("largest ulong", "A `ulong` property above the range of `long`", "*|user property a_ulong",
+         lambda it: it.message["properties"]["ulong"] >= 2**63 and adds(it, it.message["properties"]["ulong"] - 2**64)),
+    Rule("routing type of a divert for STOMP", "STOMP's `destination-type` is the routing type that a divert has set",
+         "*|header destination-type",
+         lambda it: it.beside("header _AMQ_ORIG_ADDRESS")[1] != ABSENT and it.artemis == TYPES.get(it.message.get("kind", ""))
+         and any(part.get("routing-type") == it.hind and "forwarding-address" in part
+                 for step in [*it.entries, *it.steps] for part in [step, *step.get("parameters", ())] if isinstance(part, dict))),
     Rule("decimals", "A decimal property reaches only AMQP consumers", "* a_decimal*",
          lambda it: it.hind == ABSENT and it.artemis.endswith("0.0")),
     Rule("four-byte characters", "A character above U+FFFF arrives unchanged", "message|*",
