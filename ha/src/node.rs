@@ -268,12 +268,7 @@ impl Node {
     #[inline]
     fn begin_turn(&mut self) {
         self.engine.begin_turn(self.work_budget);
-        if let Some(replication) = &self.replication {
-            self.engine.set_pair_level(replication.pair().level());
-            let identity = self.identity.as_ref();
-            self.engine
-                .set_may_be_split(identity.is_some_and(|it| replication.pair().may_be_split(it)));
-        }
+        self.pass_pair_state_to_engine();
     }
 
     fn has_merge_items(&self) -> bool {

@@ -143,6 +143,17 @@ impl Node {
         }
     }
 
+    /// At the start of a turn: gives the engine the pair's level, and whether it must keep publications (M11).
+    #[inline]
+    pub(super) fn pass_pair_state_to_engine(&mut self) {
+        if let Some(replication) = &self.replication {
+            self.engine.set_pair_level(replication.pair().level());
+            let identity = self.identity.as_ref();
+            self.engine
+                .set_may_be_split(identity.is_some_and(|it| replication.pair().may_be_split(it)));
+        }
+    }
+
     /// M12: writes the number of brokers to the journal, if the set has grown.
     pub(super) fn store_set_size(&mut self, now: Now, effects: &mut Effects) {
         let brokers = (self.replication.as_ref()).and_then(|it| it.pair().unstored_set_size());
