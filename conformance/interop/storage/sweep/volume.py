@@ -77,7 +77,8 @@ class Volume:
 
     def unmount(self, directory: str) -> None:
         """Leaves an empty mount point. Open files keep working, as after a lazy unmount."""
-        if (self.data / directory).exists():
+        # A volume that goes before its first marker was missing at the first start, which the plan leaves out.
+        if (self.data / directory / MARKER).exists():
             (self.data / directory).rename(self.path / "unmounted")
             (self.data / directory).mkdir(exist_ok=True)
             self.unmounted = directory
