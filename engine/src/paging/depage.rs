@@ -460,7 +460,10 @@ fn decode_chunk(filter: &mut PassFilter<'_>, entries: &mut Entries<'_>) -> Optio
 
 /// Ends the queue's read, and returns the position at which it began.
 pub(super) fn end_read(store: &mut Store, id: QueueId, purpose: Purpose) -> Option<Place> {
-    Some(store.queue_mut(id)?.end_read(purpose))
+    let from = store.queue_mut(id)?.end_read(purpose);
+    // The timer for due messages is off during a read, and a read whose page was deleted moves no cursor.
+    store.set_alarm(id);
+    Some(from)
 }
 
 impl Pass {

@@ -2,7 +2,11 @@
 //! Pages that cannot be read: for a moment, in part, or not at all.
 
 use hind_engine::notice::Notice;
+use hind_model::command::Outcome;
+use hind_model::message::properties::{self, Value};
 
+use crate::harness::broker::*;
+use crate::harness::management::{Ask, request};
 use crate::harness::paging::*;
 use crate::paging::basics::*;
 
@@ -87,4 +91,47 @@ fn a_page_that_cannot_be_read_for_a_moment_is_read_again_and_nothing_is_lost() {
         assert!(broker.aside.is_empty());
         assert_eq!((broker.count("q"), broker.pages_left()), (0, 0));
     }
+}
+
+#[test]
+fn a_page_that_is_deleted_during_a_read_leaves_the_timer_of_a_later_scheduled_message() {
+    let mut broker = paging();
+    broker.connect(1, "a");
+    let now = i64::try_from(broker.now.wall).expect("small");
+    for (numbers, body, delay) in [(0..5, "removed", 10_000), (5..30, "late", 60_000)] {
+        broker.send_many(1, "q", numbers);
+        let due = Value::Long(now + delay);
+        let sent = with_property(message("q", body), properties::SCHEDULED_DELIVERY, due);
+        broker.send(1, sent, routing("q"));
+    }
+    broker.told(1);
+    broker.consume(1, 1, "q", routing("q"));
+    // These two fill half of the depage window, so the scheduled messages stay in their pages.
+    let mut held = Vec::new();
+    while let told @ [_, ..] = &broker.told(1)[..] {
+        for line in told.iter().filter_map(|it| it.strip_prefix("1 ")) {
+            let (body, rest) = line.split_once(" #").expect("a delivery");
+            let delivery = rest.split(' ').next().and_then(|it| it.parse().ok());
+            match (body, delivery.expect("a number")) {
+                ("m3" | "m4", delivery) => held.push(delivery),
+                (_, delivery) => _ = broker.settle(1, 1, delivery, Outcome::Accepted),
+            }
+        }
+    }
+    let filter = format!(r#"["_AMQ_SCHED_DELIVERY = {}"]"#, now + 10_000);
+    let removal = Ask::Operation("removeMessages", &filter);
+    broker.send(1, request("queue.q", &removal), None);
+    assert_eq!(broker.count("q"), 3);
+    broker.page_answers = Some(Vec::new());
+    broker.pass(11_000);
+    let pages = broker.pages_left();
+    for delivery in held {
+        broker.settle(1, 1, delivery, Outcome::Accepted);
+    }
+    assert_eq!(broker.pages_left(), pages - 1);
+    for answer in broker.page_answers.take().expect("held") {
+        broker.input(answer);
+    }
+    broker.pass(50_000);
+    assert_eq!(broker.drain(1, 1), ["late"]);
 }
