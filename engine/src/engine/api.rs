@@ -227,7 +227,7 @@ impl Engine {
 
     /// The stored number of brokers in a set with spares; 0 if none is stored.
     #[doc(hidden)]
-    pub fn set_size(&self) -> u8 {
+    pub fn stored_set_size(&self) -> u8 {
         match self.store.cluster_entries().row(RowKey::SetSize) {
             Some(Row::SetSize(brokers)) => *brokers,
             _ => 0,

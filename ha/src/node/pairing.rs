@@ -37,7 +37,7 @@ impl Node {
         pair.know_peer_synced(self.storage.peer_synced());
         pair.know_store_level(self.storage.level());
         pair.know_oldest(self.storage.oldest());
-        pair.know_set_size(self.engine.set_size());
+        pair.know_set_size(self.engine.stored_set_size());
         let mut orders = Vec::new();
         let mut view = View {
             now: now.monotonic,

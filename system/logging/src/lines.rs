@@ -180,8 +180,8 @@ impl Announcer {
                  If a spare is gone for good, run `hind manage broker forgetAbsentBrokers`"
             )),
             Notice::KeptPublicationsWait { messages: count } => peers::KEPT_PUBLICATIONS_WAIT.line(format!(
-                "A broker of this set is absent or not merged, so {count} publications from the split brain stay kept. Subscriptions that \
-                 missed them get them when that broker is back. If it is gone for good, run `hind manage broker forgetAbsentBrokers`"
+                "A further broker of this replicated set is absent, so this broker keeps {count} publications from the split brain. \
+                 Subscriptions that missed them get them only when that broker is back. Start it; if it is gone for good, run `hind manage broker forgetAbsentBrokers`"
             )),
             Notice::UnreadableSkipped { queue, count } => messages::UNREADABLE_SKIPPED.line(format!(
                 "A browser or management operation skipped {count} messages of queue {queue}, because their page file is damaged \

@@ -63,7 +63,7 @@ subject! {
             publications that it keeps. A subscription that only its peer or an absent node has will miss further messages.",
         action: "Start that broker, or replace it. If a spare is gone for good, [remove it](../guides/ha.md#further-backups).";
     KEPT_PUBLICATIONS_WAIT = HIND5114, Warn, ends: Event,
-        meaning: "A merge has ended, but a further broker of the set is absent or not merged. The \
+        meaning: "A merge has ended, but a further broker of the set is absent. The \
             [kept publications](pairs.md#subscriptions-in-a-split-brain) reach their subscriptions only when that broker is back.",
         action: "Start that broker. If it is gone for good, [remove it](../guides/ha.md#further-backups).";
     COPY_REFUSED = HIND5120, Error, ends: Silence,

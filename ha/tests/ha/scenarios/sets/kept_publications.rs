@@ -97,7 +97,7 @@ fn m12_two_backups_count_their_absent_primary() {
     set.kill(&[A]);
     set.pass(10_000);
     assert_eq!(set.roles(), ["down", "active", "replica"]);
-    assert_eq!(set.brokers[C].node.engine().set_size(), 3);
+    assert_eq!(set.brokers[C].node.engine().stored_set_size(), 3);
 }
 
 #[test]
@@ -137,7 +137,7 @@ fn m12_the_size_is_stored_only_without_an_arbiter_and_at_level_6() {
         set.pass(10_000);
         set.restart(B);
         assert_eq!(set.roles(), ["active", "spare", "replica"]);
-        let stored = [A, C].map(|it| set.brokers[it].node.engine().set_size());
+        let stored = [A, C].map(|it| set.brokers[it].node.engine().stored_set_size());
         assert_eq!(stored, [size; 2]);
     }
 }
