@@ -22,6 +22,9 @@ use crate::simulator::settings::{LARGE_FROM, ROLE, SEGMENT};
 /// The `compare-period` of the mirrors, in ms.
 pub const COMPARE_PERIOD: u64 = 700;
 
+/// The milliseconds for which a send waits for the grouping handler.
+pub const GROUPING_TIMEOUT: u64 = 700;
+
 /// The queue for notifications, and the one for those that have expired.
 pub const AUDIT: [&str; 2] = ["audit", "audit-expired"];
 
@@ -282,7 +285,7 @@ impl File<'_> {
             "grouping-handler name='groups'",
             tag("type", if decides { "LOCAL" } else { "REMOTE" })
                 + &tag("address", "a")
-                + &tag("timeout", 700),
+                + &tag("timeout", GROUPING_TIMEOUT),
         )
     }
 

@@ -7,8 +7,10 @@ use super::case::{Case, Excuse};
 use super::removals::Removals;
 use super::{Event, Failure, Kind, Oracle, Visit, known};
 use crate::simulator::check::Violation;
+use crate::simulator::clock::MILLISECOND;
 use crate::simulator::counters::Counters;
 use crate::simulator::feature::Feature::*;
+use crate::simulator::swarm::broker_xml::GROUPING_TIMEOUT;
 use crate::simulator::swarm::scenario::Scenario;
 
 /// A violation, with what tells whether it is a known fault.
@@ -259,6 +261,14 @@ impl<'a> Verdict<'a> {
         }
     }
 
+    /// When the broker has closed a consumer at the latest. It first ends a worker's send that waits for the grouping handler.
+    fn latest_close(&self, visit: &Visit) -> u64 {
+        match visit.is_worker && self.scenario.has(GroupingHandler) {
+            true => visit.until.saturating_add(GROUPING_TIMEOUT * MILLISECOND),
+            false => visit.until,
+        }
+    }
+
     /// Checks that a group or an exclusive queue keeps its consumer while that stays, and that a grouping handler keeps a group on one node.
     fn check_groups(&mut self) {
         let (mut owners, mut nodes, visits) =
@@ -301,7 +311,7 @@ impl<'a> Verdict<'a> {
                         && !self.scenario.is_remote(visit.node);
                     it.place == visit.place
                         && (it.machine == visit.machine || is_federated)
-                        && (it.from..=it.until).contains(&at)
+                        && (it.from..=self.latest_close(it)).contains(&at)
                         && it
                             .colour
                             .is_some_and(|it| Some(it) != case.sent.message.colour)
