@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! For how long a set keeps publications for an absent broker. `ha/PROTOCOL.md`, M11 and M12.
 
+use hind_engine::notice::Notice;
 use hind_model::address::routing_type::RoutingType::Multicast;
 
 use super::*;
@@ -78,6 +79,8 @@ fn m11_a_merge_with_one_broker_leaves_the_publications_for_the_absent_third() {
         (set.brokers[B].queue_len("q"), kept(&set)),
         (Some(1), Some(1))
     );
+    let wait = Notice::KeptPublicationsWait { messages: 1 };
+    assert!(set.brokers[B].notices.contains(&wait));
     set.restart(C);
     set.pass(7_000);
     assert_eq!(kept(&set), None);
