@@ -467,6 +467,32 @@ fn a_directory_that_has_files_but_no_marker_takes_new_ones() {
     assert_eq!(bulk.execute(append(2, 0, b"new")), Some(appended(2, 3)));
 }
 
+/// The empty file is what a broker leaves if its volume goes away, and it is killed, while it creates a file.
+#[test]
+fn a_directory_that_has_lost_its_marker_takes_new_files_only_if_one_of_its_files_has_content() {
+    for (contents, is_copy) in [(&[""][..], false), (&["", "old"], true)] {
+        let root = TempDir::new().expect("a directory");
+        let directories = Directories {
+            journal: root.path().to_owned(),
+            ..directories(root.path())
+        };
+        let paging = &directories.paging;
+        fs::create_dir(paging).expect("creates");
+        let open = || Bulk::open_shared(&directories).expect("opens");
+        common(&mut open(), FileRequest::Mark(Directory::Paging));
+        fs::rename(paging, root.path().join("away")).expect("renames");
+        fs::create_dir(paging).expect("creates");
+        for (number, content) in (1..).zip(contents) {
+            fs::write(paging.join(format!("hind-page-{number}.hpg")), content).expect("writes");
+        }
+        let mut bulk = open();
+        common(&mut bulk, FileRequest::Expect(Directory::Paging));
+        let is_written = bulk.execute(append(3, 0, b"new")) == Some(appended(3, 3));
+        let files = fs::read_dir(paging).expect("lists").count();
+        assert_eq!((is_written, files), (is_copy, if is_copy { 3 } else { 0 }));
+    }
+}
+
 #[test]
 fn a_file_that_has_lost_its_name_is_not_sealed() {
     let root = TempDir::new().expect("a directory");

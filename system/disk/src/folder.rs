@@ -122,8 +122,24 @@ impl Folder {
     /// The journal refers to files of this directory: looks for signs of its volume.
     pub(super) fn expect_files(&mut self) -> Result<(), Fault> {
         self.recognise_volume()?;
+        if self.marker.has_vanished() {
+            self.delete_if_all_empty()?;
+        }
         let (path, names) = (&self.path, (self.prefix, self.suffix));
         self.marker.expect(|| has_files(path, names))
+    }
+
+    /// If the volume goes away while a file is created, that file can stay in the mount point without content. The mount point
+    /// would then pass for a copy of the directory.
+    fn delete_if_all_empty(&self) -> Result<(), Fault> {
+        let files = own_files(&self.path, (self.prefix, self.suffix))?;
+        for path in files.iter().map(fs::DirEntry::path) {
+            if fs::metadata(&path).during("stat", &path)?.len() > 0 {
+                return Ok(());
+            }
+        }
+        let mut paths = files.iter().map(fs::DirEntry::path);
+        paths.try_for_each(|path| fs::remove_file(&path).during("delete", &path))
     }
 
     /// No file is missing: marks the directory as that of its volume.
@@ -275,9 +291,8 @@ impl Folder {
     pub(super) fn patch(&mut self, number: u64, offset: u64, bytes: &[u8]) -> Result<(), Fault> {
         self.begin()?;
         self.recognise_volume()?;
-        match self.marker.admit(Content::Copy) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-            admitted => admitted.during(FIND_VOLUME, &self.path)?,
+        if self.is_volume_away()? {
+            return Ok(());
         }
         let (mut path, aside) = (self.file_path(number), self.aside_path(number));
         if !path.exists() && aside.exists() {
@@ -290,6 +305,10 @@ impl Folder {
         let mut options = OpenOptions::new();
         let file = options.write(true).create(true).truncate(false).open(&path);
         let file = file.during("open", &path)?;
+        // If the volume has gone away just now, a file with content would make its mount point look like a data directory.
+        if self.is_volume_away()? {
+            return Ok(());
+        }
         file.write_all_at(bytes, offset).during("write", &path)?;
         file.sync_data().during("sync", &path)?;
         let directory = File::open(&self.path).during("open", &self.path)?;
@@ -298,6 +317,14 @@ impl Folder {
         self.open
             .retain(|other, open| *other != number || open.unsynced);
         Ok(())
+    }
+
+    /// Whether the directory takes no patch, because its marker has gone while this process ran.
+    fn is_volume_away(&mut self) -> Result<bool, Fault> {
+        match self.marker.admit(Content::Copy) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(true),
+            admitted => admitted.map(|()| false).during(FIND_VOLUME, &self.path),
+        }
     }
 
     /// Deletes the file if there is one that was not set aside.
@@ -578,10 +605,16 @@ fn entries(directory: &Path) -> Result<Vec<fs::DirEntry>, Fault> {
     entries.during("list", directory)
 }
 
-/// Whether a directory has a file with this prefix and suffix.
-fn has_files(directory: &Path, names: (&str, &str)) -> Result<bool, Fault> {
+/// The files of a directory that have this prefix and suffix.
+fn own_files(directory: &Path, names: (&str, &str)) -> Result<Vec<fs::DirEntry>, Fault> {
     let own = |entry: &fs::DirEntry| number(names, entry.file_name().to_str()?);
-    Ok(entries(directory)?.iter().any(|it| own(it).is_some()))
+    let mut files = entries(directory)?;
+    files.retain(|it| own(it).is_some());
+    Ok(files)
+}
+
+fn has_files(directory: &Path, names: (&str, &str)) -> Result<bool, Fault> {
+    Ok(!own_files(directory, names)?.is_empty())
 }
 
 /// The number in the name of a file with this prefix and suffix.

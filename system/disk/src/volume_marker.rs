@@ -110,6 +110,15 @@ impl VolumeMarker {
         }
     }
 
+    /// Whether the directory has had a marker, and has none now.
+    pub fn has_vanished(&self) -> bool {
+        self.has_been_marked() && matches!(self.path.try_exists(), Ok(false))
+    }
+
+    fn has_been_marked(&self) -> bool {
+        (self.history.as_ref()).is_some_and(|it| matches!(it.current(), Ok(Some(_))))
+    }
+
     /// The journal refers to files in the directory. One that `has_files` without a marker is from an older release or a copy.
     pub fn expect<E>(&mut self, has_files: impl FnOnce() -> Result<bool, E>) -> Result<(), E> {
         // In this order, a volume that goes away in between does not pass for a directory without a marker.
@@ -146,11 +155,7 @@ impl VolumeMarker {
 
     /// A directory that has had a marker may be an empty mount point now.
     fn warn_if_replacing(&self) {
-        let history = self
-            .history
-            .as_ref()
-            .filter(|_| self.state == State::Unused);
-        if history.is_some_and(|it| matches!(it.current(), Ok(Some(_)))) {
+        if self.state == State::Unused && self.has_been_marked() {
             disks::VOLUME_REPLACED.log(format_args!(
                 "{} is missing, so the broker takes its directory for a new one, and writes to it. If the directory's volume is \
                  not mounted, stop the broker now and mount it: the volume would hide the new files.",
