@@ -180,6 +180,22 @@ impl<D: Deployment> Hosts<D> {
         }
     }
 
+    /// Whether a voter has a broker in the node's in-sync set that is none of its running ones.
+    pub fn has_unknown_broker_in_sync(&self, node: usize) -> bool {
+        let running =
+            (self.brokers_of(node)).filter_map(|it| it.process.as_ref()?.node().identity());
+        let voters = self
+            .arbiters
+            .get(&node)
+            .into_iter()
+            .flat_map(|it| &it.voters);
+        let votes = voters.flat_map(Voter::votes);
+        let registers = votes.filter_map(|(_, vote)| Some(&vote.accepted.as_ref()?.1));
+        registers
+            .flat_map(|it| &it.in_sync)
+            .any(|id| running.clone().all(|it| it.broker_id != *id))
+    }
+
     /// Delivers a request to a voter.
     pub(super) fn arbitrate(&mut self, step: Step, ask: Ask) {
         let now = Instant::from_nanos(self.now);

@@ -290,10 +290,7 @@ fn restart_site(world: &mut World, operator: &mut Operator) -> Result<(), Violat
         traffic::burst(world)?;
         world.assign(0, |_, _| Duty::Leave);
     }
-    if features.any(&[Spare, WipeBackup])
-        && features.has(Witness)
-        && world.oracle.incidents.has_failed(0, &[Failure::Restore])
-    {
+    if features.has(Witness) && world.oracle.incidents.has_failed(0, &[Failure::Restore]) {
         force_restored_sets(world)?;
     }
     world.wait("the main site is back", 4 * COMPARE_PERIOD, |it| {
@@ -301,13 +298,15 @@ fn restart_site(world: &mut World, operator: &mut Operator) -> Result<(), Violat
     })
 }
 
-/// Restored brokers wait for the operator if their arbiter names a third broker: a spare, or a backup that has come since the copy.
+/// Restored brokers wait for the operator if their arbiter names a third broker: a spare, or a broker that has got its id since the copy.
 /// R6 and D4 in ha/PROTOCOL.md.
 fn force_restored_sets(world: &mut World) -> Result<(), Violation> {
     world.run_for(2 * RECONNECT_MS * MILLISECOND)?;
     for node in world.scenario().nodes_of(Site::Main) {
         let mut set = world.hosts.machines_of(node);
-        if set.len() > 1 && world.hosts.active(node).is_none() {
+        let has_third = world.scenario().features.any(&[Spare, WipeBackup])
+            || world.hosts.has_unknown_broker_in_sync(node);
+        if has_third && set.len() > 1 && world.hosts.active(node).is_none() {
             faults::sort_by_records(&world.hosts, &mut set);
             world.hosts.force(set[0]);
         }
