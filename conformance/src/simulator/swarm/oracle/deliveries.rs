@@ -254,6 +254,7 @@ impl Case<'_> {
                 && !headers.properties.contains_key(GAP)
                 // The history can have it twice, each with an offset of its own.
                 && !self.may_be_routed_again()
+                && !self.is_retried_through_divert(own.at)
                 && !is_filled(),
             "gap",
             "arrived again without its gap",
