@@ -291,7 +291,7 @@ fn restart_site(world: &mut World, operator: &mut Operator) -> Result<(), Violat
         world.assign(0, |_, _| Duty::Leave);
     }
     if features.has(Witness) && world.oracle.incidents.has_failed(0, &[Failure::Restore]) {
-        force_restored_sets(world)?;
+        force_restored_sets(world, Site::Main)?;
     }
     world.wait("the main site is back", 4 * COMPARE_PERIOD, |it| {
         unsettled(&it.hosts)
@@ -300,9 +300,9 @@ fn restart_site(world: &mut World, operator: &mut Operator) -> Result<(), Violat
 
 /// Restored brokers wait for the operator if their arbiter names a third broker: a spare, or a broker that has got its id since the copy.
 /// R6 and D4 in ha/PROTOCOL.md.
-fn force_restored_sets(world: &mut World) -> Result<(), Violation> {
+pub fn force_restored_sets(world: &mut World, site: Site) -> Result<(), Violation> {
     world.run_for(2 * RECONNECT_MS * MILLISECOND)?;
-    for node in world.scenario().nodes_of(Site::Main) {
+    for node in world.scenario().nodes_of(site) {
         let mut set = world.hosts.machines_of(node);
         let has_third = world.scenario().features.any(&[Spare, WipeBackup])
             || world.hosts.has_unknown_broker_in_sync(node);

@@ -55,6 +55,8 @@ pub struct Operator {
     /// Copies of each node's disks.
     backups: BTreeMap<usize, Vec<Disk>>,
     backed_up_at: u64,
+    /// The targets of mirrors that have started with their copies in this round.
+    pub restored_targets: Vec<Site>,
 }
 
 pub fn queue(name: &str) -> Resource {
@@ -342,6 +344,9 @@ impl Operator {
             (_, true) => "mirror.target_restored",
         };
         world.hosts.counters.hit(counter);
+        if is_restored && site != Site::Main {
+            self.restored_targets.push(site);
+        }
         if is_restored
             && (site == Site::Main || site == Site::Standby && world.scenario().has(DualMirror))
         {

@@ -262,6 +262,12 @@ fn settle(world: &mut World, operator: &mut Operator, quiet_ms: u64) -> Result<(
     world.hosts.stop_faults();
     faults::reset_clocks(world);
     world.assign(0, |_, _| Duty::Leave);
+    for site in std::mem::take(&mut operator.restored_targets) {
+        let (hosts, mut nodes) = (&world.hosts, world.scenario().nodes_of(site));
+        if nodes.any(|it| hosts.active(it).is_none() && hosts.has_unknown_broker_in_sync(it)) {
+            disaster::force_restored_sets(world, site)?;
+        }
+    }
     world.wait("the brokers have settled", quiet_ms, |it| {
         match it.monitor.awaits_enabled_queue {
             true => inspection::unhealthy(&it.hosts),
