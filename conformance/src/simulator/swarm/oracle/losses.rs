@@ -315,6 +315,8 @@ impl Case<'_> {
                     && it.sent.confirmed_at < by
                     && it.has_arrived()
                     && self.precedes(it)
+                    // A value replaces another only once it is durable, and a purge can remove it before that.
+                    && !(it.copy.deliveries.is_empty() && it.has_undergone(Purge, it.sent.confirmed_at))
                     && !(it.sent.precedes_level && it.has_suffered(&[Failure::Restart], by))
             })
     }
