@@ -13,6 +13,7 @@ use bytes::Bytes;
 use hind_engine::journal;
 use hind_engine::journal::file::{FIRST_HISTORY_PAGE, HISTORY_PREFIX, is_history};
 use hind_model::id::PageId;
+use rustix::fs::{AtFlags, statat, unlinkat};
 
 use crate::page_cache::{self, RecentFiles};
 
@@ -139,7 +140,7 @@ impl Folder {
             }
         }
         let mut paths = files.iter().map(fs::DirEntry::path);
-        paths.try_for_each(|path| fs::remove_file(&path).during("delete", &path))
+        paths.try_for_each(|path| delete_if_empty(&path).during("delete", &path))
     }
 
     /// No file is missing: marks the directory as that of its volume.
@@ -305,9 +306,9 @@ impl Folder {
         let mut options = OpenOptions::new();
         let file = options.write(true).create(true).truncate(false).open(&path);
         let file = file.during("open", &path)?;
-        // If the volume has gone away just now, a file with content would make its mount point look like a data directory.
+        // If the volume has gone away just now, the file would make its mount point look like a data directory.
         if self.is_volume_away()? {
-            return Ok(());
+            return allow_missing(delete_if_empty(&path)).during("delete", &path);
         }
         file.write_all_at(bytes, offset).during("write", &path)?;
         file.sync_data().during("sync", &path)?;
@@ -615,6 +616,17 @@ fn own_files(directory: &Path, names: (&str, &str)) -> Result<Vec<fs::DirEntry>,
 
 fn has_files(directory: &Path, names: (&str, &str)) -> Result<bool, Fault> {
     Ok(!own_files(directory, names)?.is_empty())
+}
+
+/// Works on the open directory, so that a volume which returns meanwhile keeps its own file of that name.
+fn delete_if_empty(path: &Path) -> io::Result<()> {
+    let (directory, name) =
+        (path.parent().zip(path.file_name())).ok_or(io::ErrorKind::InvalidInput)?;
+    let directory = File::open(directory)?;
+    if statat(&directory, name, AtFlags::empty())?.st_size == 0 {
+        unlinkat(&directory, name, AtFlags::empty())?;
+    }
+    Ok(())
 }
 
 /// The number in the name of a file with this prefix and suffix.
