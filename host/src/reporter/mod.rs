@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Reports the broker's state to what manages its process: to systemd, and to Kubernetes as a label of its pod.
+//! Reports the broker's state to what manages its process: to systemd, to the service script, and to Kubernetes as a label of its pod.
 //!
 //! Each report has a thread that reads the [`Status`], so it goes on while the broker is stuck or restarts. The threads exist
 //! only if the environment asks for them.
 
 mod pod_label;
+mod readiness;
 mod service_state;
+mod start_marker;
 
 use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
@@ -64,6 +67,21 @@ impl Reporter {
             service_state: service_state.transpose()?,
             shared,
         })
+    }
+
+    /// Deletes the file `marker`, if it exists, when the broker serves clients or stands by.
+    ///
+    /// # Errors
+    /// The system refuses a thread.
+    #[doc(hidden)]
+    pub fn delete_when_ready(&self, marker: PathBuf) -> io::Result<()> {
+        if marker.exists() {
+            // Not joined: the exit must not wait for a disk.
+            let shared = Arc::clone(&self.shared);
+            let thread = thread::Builder::new().name("hind-started".to_owned());
+            thread.spawn(move || start_marker::run(&shared, &marker))?;
+        }
+        Ok(())
     }
 
     /// The process has reached this stage.

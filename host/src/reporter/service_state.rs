@@ -5,14 +5,12 @@ use std::time::{Duration, Instant};
 
 use hind_system::systemd::{self, NotifyState};
 use hind_web::health::Probe;
-use hind_web::status::{Replica, Role, Status};
+use hind_web::status::{Role, Status};
 
 use super::Shared;
+use super::readiness::{PERIOD_UNTIL_READY, Readiness};
 
 const PERIOD: Duration = Duration::from_secs(1);
-const PERIOD_UNTIL_READY: Duration = Duration::from_millis(10);
-/// A broker of a pair is passive for a moment before it becomes active, so without a peer it stands by only after this long.
-const STANDS_BY_AFTER: Duration = Duration::from_secs(1);
 /// A recovery or import has no time limit: a restart would only repeat it.
 const EXTENSION_MICROS: u32 = 60_000_000;
 
@@ -43,7 +41,7 @@ struct Service {
     period: Duration,
     has_watchdog: bool,
     is_ready: bool,
-    passive_since: Option<Instant>,
+    readiness: Readiness,
     /// When the watchdog was last fed, or the time limit of the start extended.
     renewed: Option<Instant>,
     text: String,
@@ -62,7 +60,7 @@ impl Service {
     fn report(&mut self, status: Option<&Status>, now: Instant) -> Vec<NotifyState<'_>> {
         let mut states = Vec::new();
         let faults = status.map(Status::faults).unwrap_or_default();
-        if !self.is_ready && status.is_some_and(|status| self.serves_or_stands_by(status, now)) {
+        if !self.is_ready && self.readiness.observe(status, now) {
             self.is_ready = true;
             states.push(NotifyState::Ready);
         }
@@ -87,18 +85,6 @@ impl Service {
             states.push(NotifyState::Status(&self.text));
         }
         states
-    }
-
-    fn serves_or_stands_by(&mut self, status: &Status, now: Instant) -> bool {
-        if status.role != Role::Passive {
-            self.passive_since = None;
-            return status.role == Role::Active;
-        }
-        let has_peer = status
-            .pair
-            .as_ref()
-            .is_some_and(|it| it.replica != Replica::Absent);
-        has_peer || now >= *self.passive_since.get_or_insert(now) + STANDS_BY_AFTER
     }
 }
 

@@ -10,7 +10,7 @@ mod reload;
 mod web;
 
 use crate::failure::{Failure, Outcome};
-use crate::instance::{Instance, InstanceArgument};
+use crate::instance::{Instance, InstanceArgument, launcher};
 use crate::print_line;
 use clap::ValueEnum;
 use hind_acceptors::acceptor::binding;
@@ -181,8 +181,14 @@ pub fn run(arguments: &Arguments) -> Outcome {
 /// A trial gets no variables, because the label of a pod would draw its original's clients.
 fn start_reporter(instance: &Instance, configuration: &Configuration) -> Result<Reporter, Failure> {
     let is_trial = configuration.loaded.settings.trial_of().is_some();
-    Reporter::start(&|name| variables::variable(instance, name).filter(|_| !is_trial))
-        .map_err(|error| Failure::new(error.to_string()))
+    let failure = |error: std::io::Error| Failure::new(error.to_string());
+    let reporter =
+        Reporter::start(&|name| variables::variable(instance, name).filter(|_| !is_trial))
+            .map_err(failure)?;
+    reporter
+        .delete_when_ready(instance.directory.join(launcher::START_MARKER))
+        .map_err(failure)?;
+    Ok(reporter)
 }
 
 /// The errors that refuse the start, followed by the warnings.

@@ -8,6 +8,9 @@ use std::path::PathBuf;
 /// `bin/artemis-service`.
 pub const SERVICE: &str = include_str!("../templates/artemis-service.sh");
 
+/// The file in an instance that [`SERVICE`] creates before a start. The script waits until the broker has deleted it.
+pub const START_MARKER: &str = "data/artemis.starting";
+
 /// `bin/artemis` for this program. A relative `etc` folder is relative to the instance.
 pub fn text(etc: &str) -> Result<String, Failure> {
     let within = |instance: &str| match etc.starts_with('/') {

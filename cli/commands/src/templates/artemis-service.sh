@@ -21,6 +21,10 @@ if [ -z "$ARTEMIS_INSTANCE" ] || { [ -f "$own/bin/artemis" ] && [ -d "$own/log" 
 fi
 
 PID_FILE="$ARTEMIS_INSTANCE/data/artemis.pid"
+# The broker deletes this file when it serves clients or stands by.
+START_MARKER="$ARTEMIS_INSTANCE/data/artemis.starting"
+# How long to wait for a start or a stop.
+WAIT_SECONDS=30
 mkdir -p "$ARTEMIS_INSTANCE/data"
 
 # A process that has ended still takes signals until its parent collects it, which a container's first process may never do.
@@ -42,12 +46,28 @@ status() {
 stop() {
     status || return 0
     kill "$@" "$pid" 2> /dev/null
-    for _ in 1 2 3 4 5; do
-        status || return 0
+    waited=0
+    while status; do
+        if [ "$waited" -ge "$WAIT_SECONDS" ]; then
+            echo "Could not stop process $pid"
+            return 1
+        fi
         sleep 1
+        waited=$((waited + 1))
     done
-    echo "Could not stop process $pid"
-    return 1
+    return 0
+}
+
+# 1 if the broker ends during its start.
+await_start() {
+    waited=0
+    while [ "$waited" -lt "$WAIT_SECONDS" ]; do
+        sleep 1
+        waited=$((waited + 1))
+        status || return 1
+        [ -e "$START_MARKER" ] || return 0
+    done
+    echo "The broker has not reported within $WAIT_SECONDS s that it is ready, so clients may not be able to connect yet. See $ARTEMIS_INSTANCE/log." >&2
 }
 
 start() {
@@ -55,6 +75,7 @@ start() {
         echo "Already running."
         return 1
     fi
+    touch "$START_MARKER"
     if [ -z "$ARTEMIS_USER" ] || [ "$(id -un)" = "$ARTEMIS_USER" ]; then
         nohup "$ARTEMIS_INSTANCE/bin/artemis" run > /dev/null 2> /dev/null &
     else
@@ -62,9 +83,10 @@ start() {
     fi
     echo $! > "$PID_FILE"
 
-    # A broker that cannot start has ended by now.
-    sleep 1
-    if ! status; then
+    await_start
+    failed=$?
+    rm -f "$START_MARKER"
+    if [ "$failed" != 0 ]; then
         echo "Could not start $service"
         return 1
     fi
