@@ -2,8 +2,9 @@
 # shellcheck shell=bash
 # Runs steps side by side: the longest first, and as many as the cores can carry by the measured times in times.txt.
 
+cores=$(nproc)
 # Hundredths of a core. The steps at idle priority get the rest, and whatever the others leave while they wait.
-capacity=$(($(nproc) * 85))
+capacity=$((cores * 85))
 # What a step counts for at least, which bounds their number and their memory; and one that has not been measured.
 load_min=15 load_unknown=50
 
@@ -35,6 +36,19 @@ running_load() {
     echo "$sum"
 }
 
+# Prints the CPU time of all cores since the boot, and the part of it that was idle or went to work at idle priority.
+cpu_ticks() { awk '$1 == "cpu" { printf "%.0f %.0f\n", $2 + $3 + $4 + $5 + $6 + $7 + $8 + $9, $3 + $5 + $6 }' /proc/stat; }
+
+# Whether less than a fifth of the next second is spare. On a slower machine than that of times.txt, each step has a higher load
+# than was measured, and too many steps at once would exceed their time limits.
+cores_are_busy() {
+    local all spare all_after spare_after
+    read -r all spare < <(cpu_ticks)
+    sleep 1
+    read -r all_after spare_after < <(cpu_ticks)
+    ((5 * (spare_after - spare) < all_after - all))
+}
+
 # Call it in a shell without other jobs. No step overtakes one that does not fit, or the busiest would be left for the end.
 run_planned() {
     local name load names
@@ -44,6 +58,8 @@ run_planned() {
         load=${measured_load[$name]:-$load_unknown}
         load=$((load < load_min ? load_min : load > capacity ? capacity : load))
         while (($(running_load) + load > capacity)); do wait -n || true; done
+        # One step for each core starts anyway, because the load may be that of other programs.
+        while (($(jobs -pr | wc -l) >= cores)) && cores_are_busy; do :; done
         eval "${planned[$name]}" &
         job_load[$!]=$load
     done

@@ -147,7 +147,7 @@ install_packagers() {
 # run_pytest ARGUMENT…: tests the program in $hind. All tests together may take $suite_seconds, and each one $test_seconds if that is set.
 run_pytest() {
     needs "$python"
-    within "${suite_seconds:-1200}" "${wrapper[@]}" "$python" -m pytest --hind="${hind:?}" --artemis="$artemis" \
+    within "${suite_seconds:-2400}" "${wrapper[@]}" "$python" -m pytest --hind="${hind:?}" --artemis="$artemis" \
         ${test_seconds:+--timeout="$test_seconds"} "$@"
 }
 

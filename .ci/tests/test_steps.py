@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The results of steps that meet the gate's deadline."""
+"""The schedule of steps, and the results of those that meet the gate's deadline."""
 
 import os
 import subprocess
@@ -34,3 +34,16 @@ def test_the_deadline_leaves_out_the_steps_of_subjects_but_not_those_of_every_ru
 def test_a_failed_test_or_a_hang_fails_the_run_despite_a_deadline(tmp_path, step):
     done = run(tmp_path, step)
     assert done.stdout.endswith("steps: 1 passed, 1 failed, 0 skipped\n") and done.returncode == 1
+
+
+@pytest.mark.parametrize(("spare", "first", "second"), [
+    (10, "sleep 3; touch ended", "test -e ended"),
+    (30, "read -r _ <pipe", "echo >pipe")], ids=["busy", "spare"])
+def test_a_further_step_starts_only_while_the_cores_have_spare_time(tmp_path, spare, first, second):
+    os.mkfifo(tmp_path / "pipe")
+    done = run(tmp_path, f"""cores=1 capacity=1000
+        cpu_ticks() {{ echo $((SECONDS * 100)) $((SECONDS * {spare})); }}
+        plan a within 60 sh -c 'cd {tmp_path}; {first}'
+        plan b within 60 sh -c 'cd {tmp_path}; {second}'
+        run_planned""")
+    assert done.stdout.endswith("steps: 3 passed, 0 failed, 0 skipped\n")

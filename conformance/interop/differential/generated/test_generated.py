@@ -18,6 +18,7 @@ from support.paths import REPOSITORY
 
 
 @pytest.mark.hind_only
+@pytest.mark.timeout(1800)  # It plays every history, which takes minutes of CPU time on a slow machine.
 def test_hind_answers_as_artemis_did(hind, artemis):
     histories, answers = zip(*recorded.load(), strict=True)
     assert list(histories[:len(FAULTS)]) == FAULTS, "faults.py has changed; record Artemis's answers again"
