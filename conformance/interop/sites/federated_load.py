@@ -32,12 +32,14 @@ class SubscriptionLedger(Ledger):
     def __init__(self, path: Path) -> None:
         super().__init__([path])
         self.deliveries: dict[tuple[str, int], list[tuple[float, str]]] = defaultdict(list)
+        self.arrivals: dict[str, list[int]] = defaultdict(list)  # subscription → its messages in order, with second copies
         self.cuts: dict[str, float] = {}  # connection → when it ended
 
     def enter(self, kind: str, stream: str, number: str, *rest: str) -> None:
         super().enter(kind, stream, number, *rest)
         if kind == "got":
             self.deliveries[stream, int(number)].append((float(rest[0]), rest[1]))
+            self.arrivals[stream].append(int(number))
 
     def missing(self, subscription: str, since: float, until: float) -> list[int]:
         return [number for number, it in self.acked[TOPIC].items() if since <= it.sent_at < until and (subscription, number) not in self.got]
@@ -135,15 +137,28 @@ class Load:
             self.may_publish.set()
 
     def await_all(self) -> None:
-        """Waits until each subscription has every message that has been confirmed so far. A backlog may take long, but must shrink."""
+        """Waits until each subscription has every confirmed message that has been sent so far."""
         now = time.monotonic()
+        for name in self.subscriptions:
+            while missing := self.ledger.read().missing(name, self.since, now):
+                self.await_backlog(name, missing, now)
 
-        def lost() -> dict[str, list[int]]:
-            return {name: numbers for name in self.subscriptions if (numbers := self.ledger.read().missing(name, self.since, now))}
+    def await_backlog(self, name: str, missing: list[int], until: float) -> None:
+        """A backlog may take long, but must shrink. It can begin with second copies, so each message from before `until` is progress.
 
-        while before := lost():
-            summary = {name: (len(it), it[:10]) for name, it in before.items()}
-            wait_until(lambda: lost() != before, SECONDS, f"the arrival of the missing messages {summary}", pause=0.2)
+        A poll reads only the new arrivals, because a scan of the whole ledger would starve the subscribers' threads.
+        """
+        arrivals, acked = self.ledger.arrivals[name], self.ledger.acked[TOPIC]
+        seen = len(arrivals)
+
+        def has_shrunk() -> bool:
+            nonlocal seen
+            self.ledger.read()
+            new, seen = arrivals[seen:], len(arrivals)
+            return any(number in acked and acked[number].sent_at < until for number in new)
+
+        while missing := [number for number in missing if (name, number) not in self.ledger.got]:
+            wait_until(has_shrunk, SECONDS, f"the arrival of {len(missing)} missing messages of {name}, such as {missing[:10]},", pause=0.2)
 
     def end(self) -> None:
         self.ended.set()
