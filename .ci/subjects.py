@@ -12,6 +12,7 @@ import sys
 import tomllib
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
+from functools import cache
 from pathlib import Path
 from typing import NamedTuple
 
@@ -117,14 +118,12 @@ class Table:
         self.budgets = {name: Budget(name, **values) for name, values in settings["budgets"].items()}
         self.subjects = {name: Subject(name, **values) for name, values in settings["subjects"].items()}
         self.steps = [Step(int(seconds), int(cpu), name) for seconds, cpu, name in rows(TIMES, 3)]
-        self.subjects_of_steps: dict[str, str | None] = {}
-
-    def subject_of(self, step: str) -> str | None:
-        """The subject with the longest name that the step's name begins with."""
         # One choice asks for each step's subject once for every subject.
-        if step not in self.subjects_of_steps:
-            self.subjects_of_steps[step] = max((name for name in self.subjects if is_below(step, name)), key=len, default=None)
-        return self.subjects_of_steps[step]
+        self.subject_of = cache(self.find_subject)
+
+    def find_subject(self, step: str) -> str | None:
+        """The subject with the longest name that the step's name begins with."""
+        return max((name for name in self.subjects if is_below(step, name)), key=len, default=None)
 
     def named(self, words: list[str]) -> list[str]:
         """A word names a subject, and those below it."""
