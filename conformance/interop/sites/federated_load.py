@@ -139,8 +139,9 @@ class Load:
     def await_all(self) -> None:
         """Waits until each subscription has every confirmed message that has been sent so far."""
         now = time.monotonic()
-        for name in self.subscriptions:
-            while missing := self.ledger.read().missing(name, self.since, now):
+        # A message that is confirmed during a wait counts for all subscriptions.
+        while lost := {name: numbers for name in self.subscriptions if (numbers := self.ledger.read().missing(name, self.since, now))}:
+            for name, missing in lost.items():
                 self.await_backlog(name, missing, now)
 
     def await_backlog(self, name: str, missing: list[int], until: float) -> None:
